@@ -1,6 +1,6 @@
 // Counts an event once, for every API. The first row of the event's transaction creates a marker, which
-// is a key with a TTL. Stored markers must stay recognizable, so their names must never change. See
-// docs/guides/count-once.md#markers-of-events.
+// is a key with a TTL. Stored markers must stay recognizable, so their names must never change. The
+// name is `once:` and a hash of the event's ID, and the value is a hash of the ID and the call's keys.
 import { Buffer } from 'node:buffer';
 import { hash as digestOf } from 'node:crypto';
 import type { RowOperation } from './operation.ts';

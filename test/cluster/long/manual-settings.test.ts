@@ -22,6 +22,11 @@ const NAMESPACES = [SYSTEM, 'argocd', 'custom', 'demo', 'limits', 'members', 'sh
 /** One member with the operator's defaults: TLS and the user `default`. */
 const SMALL = { replicas: 1, allowAnonymous: false };
 const NAME = 'counters';
+const SUSPENDED_BACKUP = {
+  schedule: '0 2 * * *',
+  suspend: true,
+  destination: { volume: { claimName: 'backups' } },
+};
 
 const it = requires('expendableNodes', 'openssl', 'valkey');
 const limits = new ManualReader('limits');
@@ -63,6 +68,26 @@ function untilMatches(reader: ManualReader, object: string, expected: object): P
         () => false,
       ),
   );
+}
+
+/** Replaces a claim by one without labels or annotations, which has the same volume. */
+async function recreateClaim(reader: ManualReader, name: string): Promise<void> {
+  const { spec } = (await get(reader, `pvc/${name}`)) as { spec: { volumeName: string } };
+  const patchVolume = (change: object) =>
+    kubectl(
+      'patch',
+      `pv/${spec.volumeName}`,
+      '--type=merge',
+      '-p',
+      JSON.stringify({ spec: change }),
+    );
+  await patchVolume({ persistentVolumeReclaimPolicy: 'Retain' });
+  await reader.kubectl('delete', `pvc/${name}`);
+  await patchVolume({ claimRef: null });
+  const metadata = { name, namespace: reader.namespace };
+  await apply({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec });
+  await untilMatches(reader, `pvc/${name}`, { status: { phase: 'Bound' } });
+  await patchVolume({ persistentVolumeReclaimPolicy: 'Delete' });
 }
 
 /** Runs a script in a pod with the containers and volumes of a block, and returns its output. */
@@ -305,6 +330,22 @@ describe('the data stays', () => {
     await reader.follow('adopt-cluster-id');
     await expectData();
   });
+
+  for (const backup of [SUSPENDED_BACKUP, undefined]) {
+    it(`when only the PersistentVolumes remain, ${backup ? 'with' : 'without'} backups`, async () => {
+      const { clusterID: ID = '' } = await reader.status();
+      await reader.kubectl('delete', 'ac/counters', '--cascade=foreground');
+      await recreateClaim(reader, 'data-counters-0');
+      const marks = sample('atomicraft.dev/cluster-id=ID', { '{0,1,2}': '0', '=ID': `=${ID}` });
+      await reader.type(backup ? marks : marks.replace(/^kubectl annotate .*/m, ''));
+      await reader.apply({ ...SMALL, backup, tls: { mode: 'Require' } });
+      if (backup) {
+        await reader.conditionIs('Stalled', 'True/ForeignDisks');
+        await reader.follow('adopt-cluster-id');
+      }
+      await expectData();
+    });
+  }
 
   it('in a larger volume', async () => {
     await reader.follow('"size": "20Gi"');

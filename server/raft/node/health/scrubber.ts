@@ -16,7 +16,10 @@ const OFFER_CHECK_INTERVAL_MS = 5_000;
 
 type ScrubberDependencies = NodeContext & {
   readonly scrub: StorageScrub;
-  /** The pause between two passes; 0 disables periodic passes. */
+  /**
+   * The pause between two passes; 0 disables periodic passes. A pass reads through the page cache,
+   * so it can notice a fault of the disk late.
+   */
   readonly intervalMs: number;
   /** Saves a snapshot from memory. */
   readonly save: () => Promise<void>;
