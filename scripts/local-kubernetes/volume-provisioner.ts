@@ -24,7 +24,10 @@ type Claim = KubernetesObject & {
 };
 
 type Volume = KubernetesObject & {
-  readonly spec: { readonly capacity: { readonly storage: string } };
+  readonly spec: {
+    readonly capacity: { readonly storage: string };
+    readonly persistentVolumeReclaimPolicy?: string;
+  };
   readonly status?: { readonly phase?: string };
 };
 
@@ -84,9 +87,9 @@ async function expand(claim: Claim): Promise<void> {
   await api.patch(CLAIMS, key, { body: expanded, subresource: 'status' });
 }
 
-async function reclaim({ metadata, status }: Volume): Promise<void> {
+async function reclaim({ metadata, spec, status }: Volume): Promise<void> {
   if (metadata.annotations?.['pv.kubernetes.io/provisioned-by'] !== PROVISIONER) return;
-  if (status?.phase !== 'Released') return;
+  if (status?.phase !== 'Released' || spec.persistentVolumeReclaimPolicy === 'Retain') return;
   rmSync(join(RUN_FOLDER, 'volumes', metadata.name), { recursive: true, force: true });
   await api.delete(VOLUMES, { name: metadata.name });
 }
