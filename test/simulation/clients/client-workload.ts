@@ -179,7 +179,7 @@ export class ClientWorkload {
     if (choice < 0.75) return () => single(this.#compareExchange(key, this.#unique()));
     const counter = this.#pick(COUNTERS);
     if (choice < 0.8) return this.#read([counter]);
-    return () => single(this.#compareExchange(counter, this.#lastSeen(counter) + 1n));
+    return () => single(this.#compareExchange(counter, successorOf(this.#lastSeen(counter))));
   }
 
   #drawNamed(): () => CounterOperation {
@@ -297,7 +297,7 @@ export class ClientWorkload {
       // The sum overflows if the value is positive, and exceeds the bound otherwise.
       { type: 'add', key, delta: INT64_MAX, max: 0n },
       { type: 'exchange', key, value: 3n, ttlMs, ifAbsent: this.#random.chance(0.7) },
-      this.#compareExchange(key, seen + 1n),
+      this.#compareExchange(key, successorOf(seen)),
       { type: 'delete', key, expectedValue: this.#random.chance(0.5) ? seen : undefined },
       { type: 'expire', key, ttlMs },
       { type: 'add', key, delta: 0n, ttlMs },
@@ -336,6 +336,11 @@ export class ClientWorkload {
 
 function single(operation: Operation): CounterOperation {
   return { type: 'write', operations: [operation], transaction: false };
+}
+
+/** A draw can fill a counter, and a client cannot send a larger value. */
+function successorOf(value: bigint): bigint {
+  return value < INT64_MAX ? value + 1n : value;
 }
 
 function storedBy(operation: RowOperation): bigint | undefined {
