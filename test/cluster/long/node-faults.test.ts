@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import { ANNOTATIONS } from '../../../operator/api/names.ts';
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
@@ -163,10 +164,21 @@ describe('another storage class', () => {
           await roaming.ready(3);
         });
       });
+      const claims = [0, 1, 2].map((ordinal) => `data-roaming-${String(ordinal)}`);
       const classes = '-o=jsonpath={.items[*].spec.storageClassName}';
-      expect(
-        await roaming.kubectl('get', 'pvc', '-l=atomicraft.dev/cluster=roaming', classes),
-      ).toBe('node-bound node-bound node-bound');
+      expect(await roaming.kubectl('get', 'pvc', ...claims, classes)).toBe(
+        'node-bound node-bound node-bound',
+      );
+      // If the spare has voted, its volume is kept like that of any removed member.
+      await roaming.eventually("the spare's volume is deleted or quarantined", async () => {
+        const spare = await roaming.kubectl(
+          'get',
+          'pvc/data-roaming-3',
+          '--ignore-not-found',
+          '-o=json',
+        );
+        return spare === '' || spare.includes(ANNOTATIONS.quarantinedAt);
+      });
     },
     10 * MINUTES,
   );
