@@ -1,8 +1,9 @@
 import { customResourceDefinitions } from '../../../scripts/crds/crd.ts';
-import { ANNOTATIONS, LABELS } from '../../../operator/api/names.ts';
+import { ANNOTATIONS, LABELS, OPERATOR } from '../../../operator/api/names.ts';
 import { applyServerSide, kubectl } from './kubectl.ts';
 
 const CRDS = customResourceDefinitions().map(({ metadata }) => `crd/${metadata.name}`);
+const OWNED = 'statefulsets,jobs,services,poddisruptionbudgets,serviceaccounts,configmaps';
 const GUARDED = `--selector=${LABELS.guarded}`;
 
 /** Installs the operator's CRDs; resolves when they are established. */
@@ -19,6 +20,9 @@ export async function deleteCrds(): Promise<void> {
   const confirmation = `${ANNOTATIONS.confirmDeletion}=true`;
   await kubectl('annotate', 'crd,namespace', GUARDED, '--overwrite', confirmation);
   await kubectl('delete', ...CRDS, '--ignore-not-found');
+  // The garbage collector learns of a new CRD within 30 seconds. If it is gone by then, its objects' dependents stay.
+  const managed = `--selector=${LABELS.managedBy}=${OPERATOR}`;
+  await kubectl('delete', OWNED, '--all-namespaces', managed, '--ignore-not-found');
   const kinds = 'validatingadmissionpolicy,validatingadmissionpolicybinding';
   // With a selector that matches nothing, kubectl 1.30 would print the empty list as an object.
   const names = await kubectl('get', kinds, 'atomicraft-removals', '--ignore-not-found', '-o=name');
