@@ -1,6 +1,7 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../api/atomic-backup.ts';
+import { LABELS, ordinalOf } from '../api/names.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import { CLAIMS } from '../resources/resource-types.ts';
+import { CLAIMS, PODS } from '../resources/resource-types.ts';
 import type { ClaimObject, ClusterObjects } from '../observation/kubernetes-objects.ts';
 import { claimView } from '../observation/kubernetes-view.ts';
 import type { Observed, RestoreView } from '../observation/observed.ts';
@@ -47,6 +48,7 @@ export async function observeRestore(
       .flatMap((claim) => claimView(objects, claim, owner) ?? [])
       .sort((a, b) => a.ordinal - b.ordinal);
   const { volumes, backupName } = cluster.spec.bootstrap?.restoreFrom ?? {};
+  const source = volumes?.clusterName ?? name;
   const backup =
     backupName === undefined
       ? undefined
@@ -56,8 +58,18 @@ export async function observeRestore(
   for (const job of await runner.list()) jobs.push(await runner.track(job));
   return {
     claims: claimsOf(name),
-    copies: volumes === undefined ? [] : claimsOf(volumes.clusterName ?? name),
+    copies: volumes === undefined ? [] : claimsOf(source),
+    sourcePods: source === name ? [] : await podOrdinals(api, namespace, source),
     backup: backup && (backup.status ?? {}),
     jobs,
   };
+}
+
+async function podOrdinals(
+  api: KubernetesApi,
+  namespace: string,
+  name: string,
+): Promise<readonly number[]> {
+  const { items } = await api.list(PODS, { namespace, labelSelector: `${LABELS.cluster}=${name}` });
+  return items.flatMap(({ metadata }) => ordinalOf(name, metadata.name) ?? []);
 }

@@ -115,6 +115,8 @@ export type RestoreView = {
   readonly claims: readonly ClaimView[];
   /** The copied claims. They are the same as `claims` if the copied cluster has the same name. */
   readonly copies: readonly ClaimView[];
+  /** The ordinals of the copied cluster's pods, if it has another name. */
+  readonly sourcePods: readonly number[];
   /** The status of the AtomicBackup to restore; undefined if there is no such object. */
   readonly backup: BackupStatus | undefined;
   readonly jobs: readonly ObservedJob[];

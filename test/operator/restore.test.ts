@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_BACKUP, type BackupStatus } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../../operator/api/atomic-cluster.ts';
-import { ANNOTATIONS } from '../../operator/api/names.ts';
+import { ANNOTATIONS, commonLabels } from '../../operator/api/names.ts';
 import {
   CLAIMS,
   PODS,
@@ -220,6 +220,26 @@ describe('a restore from copied volumes', () => {
     expect(restored().message).toMatch(
       /index 11 from the volume data-old-1; warning: data-old-2 cannot be used/,
     );
+  });
+
+  it('reads no volume until the pods of the other cluster have stopped', async () => {
+    const { api } = run.kubernetes;
+    const pod = { namespace: 'demo', name: 'old-1' };
+    api.put(PODS, { metadata: { ...pod, labels: commonLabels('old') } });
+    // Neither of these uses one of the volumes.
+    for (const name of ['old-3', 'old-backup-1'])
+      api.put(PODS, { metadata: { ...pod, name, labels: commonLabels('old') } });
+    run.copyVolumes('old', [copiedDisk(0), copiedDisk(1, NEWER), copiedDisk(2)]);
+    run.create({ volumes: { clusterName: 'old', allowStale: true } });
+    await wait(60);
+    expect(run.kubernetes.condition('Ready')?.message).toContain(
+      'the pod old-1 still uses data-old-1: stop it with kubectl atomic hibernate old -n demo',
+    );
+    expect(jobsCreated()).toBe(0);
+
+    api.remove(PODS, pod);
+    await run.untilReady();
+    expect([...run.jobs.staged]).toEqual([['data-c0-0', copiedDisk(1).peerId]]);
   });
 
   it.each([1, 3, 5])(

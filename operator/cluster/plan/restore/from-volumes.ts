@@ -1,7 +1,8 @@
 import type { RestoreSource } from '../../../api/cluster/backup-spec.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
-import { claimName } from '../../../api/names.ts';
+import { claimName, podName } from '../../../api/names.ts';
 import type { Plan } from '../action.ts';
+import { gate } from '../waiting.ts';
 import { selectCopy } from './select-copy.ts';
 import { planStaging } from './staging.ts';
 import { desiredJob, failure, planJobs, planOtherJobs, step, type Restoring } from './steps.ts';
@@ -26,7 +27,23 @@ export function planFromVolumes(
       ? planStaging(observed, { ordinal: source.ordinal, from, occupied: copies })
       : planStaging(observed, { ordinal: 0, from, occupied: [] });
   }
-  return planSelection(observed, copies, { clusterName, allowStale });
+  return (
+    planSourcePods(observed, copies, clusterName) ??
+    planSelection(observed, copies, { clusterName, allowStale })
+  );
+}
+
+/** A server locks its data, so the selection would skip its volume, which may be the newest. */
+function planSourcePods(
+  { namespace, restore }: Restoring,
+  copies: readonly ClaimView[],
+  clusterName: string,
+): Plan | undefined {
+  const used = copies.find(({ ordinal }) => restore.sourcePods.includes(ordinal));
+  if (used === undefined) return undefined;
+  const [pod, claim] = [podName(clusterName, used.ordinal), claimName(clusterName, used.ordinal)];
+  const command = `kubectl atomic hibernate ${clusterName} -n ${namespace}`;
+  return gate('Restore', `the pod ${pod} still uses ${claim}: stop it with ${command}`);
 }
 
 function planSelection(
