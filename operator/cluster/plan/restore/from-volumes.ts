@@ -43,7 +43,8 @@ function planSourcePods(
   if (used === undefined) return undefined;
   const [pod, claim] = [podName(clusterName, used.ordinal), claimName(clusterName, used.ordinal)];
   const command = `kubectl atomic hibernate ${clusterName} -n ${namespace}`;
-  return gate('Restore', `the pod ${pod} still uses ${claim}: stop it with ${command}`);
+  const remedy = `stop it with ${command}, and check its node if it stays Terminating`;
+  return gate('Restore', `the pod ${pod} still uses ${claim}: ${remedy}`);
 }
 
 function planSelection(

@@ -12,10 +12,7 @@ import { RepeatLimit, type RepeatRule } from '../../../../common/logging/log-lim
 /** The message of an audit line. Neither the logger's level nor its rate limit may drop it. */
 export const AUDIT_MESSAGE = 'administrative call';
 
-/**
- * The operator and monitoring tools send the same queries every few seconds. Without TLS, an
- * administrator can thereby keep its queries out of the log.
- */
+/** The operator and monitoring tools send the same queries every few seconds. */
 const QUERIES: RepeatRule = { linesMax: 1, intervalMs: 600_000, keysMax: 1_024, whenFull: 'log' };
 const TEXT_LENGTH_MAX = 1_024;
 
