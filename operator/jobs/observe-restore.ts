@@ -59,17 +59,21 @@ export async function observeRestore(
   return {
     claims: claimsOf(name),
     copies: volumes === undefined ? [] : claimsOf(source),
-    sourcePods: source === name ? [] : await podOrdinals(api, namespace, source),
+    sourcePods: await sourcePodsOf(cluster, source, api),
     backup: backup && (backup.status ?? {}),
     jobs,
   };
 }
 
-async function podOrdinals(
+async function sourcePodsOf(
+  { namespace, name }: Cluster,
+  source: string,
   api: KubernetesApi,
-  namespace: string,
-  name: string,
 ): Promise<readonly number[]> {
-  const { items } = await api.list(PODS, { namespace, labelSelector: `${LABELS.cluster}=${name}` });
-  return items.flatMap(({ metadata }) => ordinalOf(name, metadata.name) ?? []);
+  if (source === name) return [];
+  const { items } = await api.list(PODS, {
+    namespace,
+    labelSelector: `${LABELS.cluster}=${source}`,
+  });
+  return items.flatMap(({ metadata }) => ordinalOf(source, metadata.name) ?? []);
 }
